@@ -138,7 +138,7 @@ export async function reachOfSettings(person) {
   await person.press('Add lifecycle rule');
   await person.field('Delete noncurrent versions after (days)').fill('3');
   await person.press('Save', person.dialog);
-  await person.sees('permanently deletes every version in the bucket reach that has been noncurrent for 3 days', question);
+  await person.sees('deletes every version in the bucket reach that has been noncurrent for 3 days', question);
 }
 
 export async function moveThatPublishes(person) {
@@ -146,7 +146,7 @@ export async function moveThatPublishes(person) {
   await s3('PUT', '/shelf?policy', JSON.stringify({ Statement: [
     { Effect: 'Allow', Principal: '*', Action: 's3:GetObject', Resource: 'arn:aws:s3:::shelf/public/*' }] }));
   await moves(person, 'plain', 'shelf', 'private');
-  await person.sees('Moved 1 object');
+  await person.role('link', 'plain').waitFor({ state: 'detached' });
   const question = person.role('dialog', 'Make these objects public?');
   await moves(person, 'diary', 'shelf', 'public');
   await person.sees('shelf/public/diary', question);

@@ -53,7 +53,8 @@ def test_one_retention_wins(c):
     c.put("revised-lock", "a", b"a")
 
     def retain(year, revision, host=0):
-        body = f"<Retention><Mode>GOVERNANCE</Mode><RetainUntilDate>{year}-01-01T00:00:00Z</RetainUntilDate></Retention>"
+        until = f"<RetainUntilDate>{year}-01-01T00:00:00Z</RetainUntilDate>"
+        body = f"<Retention><Mode>GOVERNANCE</Mode>{until}</Retention>"
         headers = {HEADER: revision, "x-amz-bypass-governance-retention": "true"}
         return c.request("PUT", "/revised-lock/a?retention", body, headers, host=host).status
 

@@ -3,7 +3,6 @@
 // No step can lose an object. A copy never replaces one. A move deletes its source only after the server has confirmed
 // the copy, and only if the source is still what was copied. It keeps the lock, or leaves the object alone.
 import { all, head, inspect, leaf, pages, queryOf, s3, s3Xml, tag, text } from '../api.js';
-import { readState } from '../buckets/badges.js';
 import { bytes, decode, encode, rawOf, shown } from '../format.js';
 import { destinationGuard, isLocked, lockKeeper } from './protection.js';
 import { ask, field, fill, h, input, nameList, notify } from '../ui.js';
@@ -148,9 +147,10 @@ function isAmong(routes, place) {
 async function carryAll(routes, move, signal, status) {
   if (routes.some(([, target]) => isAmong(routes, target))) throw new Error(say.intoItself);
   const pairs = pairsOf(routes);
-  const { locked: locks, public: rights } = await readState(routes[0][1].bucket);
-  const guard = destinationGuard(routes[0][1].bucket, rights);
-  const keepLock = lockKeeper(routes[0][1].bucket);
+  const { bucket } = routes[0][1];
+  const { locked: locks, public: rights } = (await inspect(`buckets${queryOf({ bucket })}`))[bucket] ?? {};
+  const guard = destinationGuard(bucket, rights);
+  const keepLock = lockKeeper(bucket);
   const reasons = [];
   let [done, left] = [0, 0];
   const summary = () => (move ? say.moved : say.copied)(done);

@@ -24,7 +24,9 @@ export const protectionBadges = state => [isLocked(state) && badge(say.locked, '
   state.public in words.object.publicBadges && badge(words.object.publicBadges[state.public], 'warn')];
 
 const readDefault = async bucket => {
-  const usual = await s3Xml('GET', { bucket }, { 'object-lock': '' }).catch(() => null);
+  const usual = await s3Xml('GET', { bucket }, { 'object-lock': '' }).catch(error => {
+    if (![403, 404].includes(error.status)) throw error;
+  });
   const days = usual && Number(text(usual, 'Days')) + 365 * text(usual, 'Years');
   return days ? { days, mode: text(usual, 'Mode') } : null;
 };
@@ -32,14 +34,13 @@ const readDefault = async bucket => {
 // Returns a function that asks, once for each reason, before a copy in this bucket becomes public or gets the
 // bucket's default retention. `rights` are those of anonymous clients in the bucket.
 export function destinationGuard(bucket, rights) {
-  const settings = readDefault(bucket);
   const isPublic = async key => (await inspect(`buckets${queryOf({ bucket, key })}`))[bucket]?.public?.read;
-  let publishing, locking;
+  let settings, publishing, locking;
   return async (source, target) => {
     if (rights?.read && !publishing && await isPublic(target.key) && (await readProtection(source)).public !== 'all')
       publishing ??= confirmed(say.publishTitle, h('p', say.publish(`${bucket}/${shown(target.key)}`)), say.goOn);
     await publishing;
-    const usual = source.bucket !== bucket && await settings;
+    const usual = source.bucket !== bucket && await (settings ??= readDefault(bucket));
     if (usual) locking ??= confirmed(say.lockTitle, h('p', say.locks(bucket, usual.mode, usual.days)), say.goOn);
     await locking;
   };
@@ -48,7 +49,7 @@ export function destinationGuard(bucket, rights) {
 // Returns a function that gives the headers with which a copy in this bucket keeps a version's lock. The bucket's default
 // retention applies instead if it is at least as strict. If a lock cannot be read, the person is asked once.
 export function lockKeeper(bucket) {
-  const settings = readDefault(bucket);
+  const settings = readDefault(bucket).catch(() => null);
   let consent;
   return async ({ retention, legal_hold: hold }, name) => {
     if (retention === undefined || hold === undefined)

@@ -86,7 +86,8 @@ export const bucketsWords = {
     publish: place => `Anyone who can reach the server may be able to download ${place} without credentials. `
       + 'Your answer holds for all the chosen objects.',
     lockTitle: 'Lock these objects?',
-    locks: (bucket, mode, n) => `The bucket ${bucket} locks each new object for ${days(n)}, in ${mode.toLowerCase()} mode.`,
+    locks: (bucket, mode, n) =>
+      `The bucket ${bucket} locks each new object for ${days(n)}, in ${mode.toLowerCase()} mode.`,
     goOn: 'Go on',
     locked: 'Locked',
     retention: 'Retention',
