@@ -123,6 +123,9 @@ static inline bool pool_is_removed(const struct cluster_map *map, unsigned pool)
 _must_check_ int cluster_map_build(const struct config *s, struct cluster_map **ret_map,
                                    struct config_error *ret_error);
 void cluster_map_free(struct cluster_map *map);
+static inline void cluster_map_freep(struct cluster_map **map) {
+  cluster_map_free(*map);
+}
 
 /* These serve the other makers of maps. cluster_map_text returns a string that lives as long as the
  * map. */

@@ -256,6 +256,9 @@ void config_print(const struct config *s, void *stdio_file);
 
 /* NULL is allowed. Secrets are wiped. */
 void config_free(struct config *s);
+static inline void config_freep(struct config **s) {
+  config_free(*s);
+}
 
 /* Keeps the present remotes, webhooks, providers and encryption keys of `s` allocated across a
  * reload. Any thread may pass the result to config_unpin. It is NULL for the lists of the start,

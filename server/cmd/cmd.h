@@ -6,7 +6,6 @@
 #include <jansson.h>
 
 #include "config/cluster_map.h"
-#include "config/config.h"
 #include "server/client/admin_client.h"
 #include "server/client/sentence.h"
 
@@ -74,14 +73,6 @@ cmd_fn cmd_bench_codec, cmd_bench_system, cmd_version, cmd_help;
 /* Checks what config/ cannot know: that every pool's technique is proven for its k and m, and that
  * this CPU has the XOR kernel. It fills `err` as config_load does. */
 _must_check_ int cmd_check_pools(const struct config *s, struct config_error *err);
-
-static inline void config_freep(struct config **s) {
-  config_free(*s);
-}
-
-static inline void cluster_map_freep(struct cluster_map **map) {
-  cluster_map_free(*map);
-}
 
 /* Walks the drives of a status. */
 #define foreach_drive(doc, host, drive)                                                   \
