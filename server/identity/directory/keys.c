@@ -413,7 +413,7 @@ _waits_ bool keys_change(struct txn *t) {
   if (!key_existing(t, action, &old)) return false;
   struct revision expiry = {"none"};
   if (old.expires_ms)
-    snprintf(expiry.text, sizeof expiry.text, "%s", time_iso(old.expires_ms).text);
+    snprintf(expiry.text, sizeof expiry.text, "%.32s", time_iso(old.expires_ms).text);
   if (!revision_is_expected(t->r.req, expiry))
     return txn_refuse(t, DIRECTORY_STALE, "the key's expiry has changed since it was read");
   secret_try_open(t, &old);
