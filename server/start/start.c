@@ -202,6 +202,13 @@ static int start_dirs(struct start *st) {
   minio_variables_note(st->ignores_minio ? "these drives were first started without them" : nullptr,
                        st->notes);
   st->minio &= !st->ignores_minio;
+  if (st->ignores_minio)
+    return minio_env_auto_encryption(
+        false,
+        "nothing would be encrypted, because these drives were first started without MinIO's "
+        "variables. Unset it, or give the host a configuration file with encryption.keys; `kofn "
+        "config fields encryption` describes them",
+        &(bool){}, st->error);
   return use == DIRS_VOLUMES ? volumes_open(&st->dirs, &st->drives, st->error) : 0;
 }
 

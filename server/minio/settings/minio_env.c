@@ -378,15 +378,15 @@ static int cipher_key_add(struct config *s, const struct minio_value *v, struct 
                       v->name);
 }
 
-static int auto_encryption_set(struct config *s, struct config_error *e) {
+int minio_env_auto_encryption(bool has_key, const char *lack, bool *ret_on,
+                              struct config_error *e) {
   _cleanup_(minio_value_free) struct minio_value v = {""};
   int err = minio_value_read("MINIO_KMS_AUTO_ENCRYPTION", &v, e);
   if (err == 0 && !v.text) err = minio_value_read("MINIO_SSE_AUTO_ENCRYPTION", &v, e);
   if (err < 0 || !v.text) return err;
-  if (minio_parse_bool(v.text, &s->encryption.automatic) < 0)
+  if (minio_parse_bool(v.text, ret_on) < 0)
     return start_refuse(e, "environment: %s: must be on or off", v.name);
-  if (!s->encryption.automatic || s->encryption.key_count > 0) return 0;
-  return start_refuse(e, "environment: %s: needs a key in MINIO_KMS_SECRET_KEY", v.name);
+  return *ret_on && !has_key ? start_refuse(e, "environment: %s: %s", v.name, lack) : 0;
 }
 
 int minio_env_add_keys(struct config *s, struct start_notes *notes,
@@ -395,5 +395,8 @@ int minio_env_add_keys(struct config *s, struct start_notes *notes,
   int err = root_add(s, notes, ret_error);
   if (err == 0) err = minio_value_read("MINIO_KMS_SECRET_KEY", &key, ret_error);
   if (err == 0 && key.text) err = cipher_key_add(s, &key, ret_error);
-  return err < 0 ? err : auto_encryption_set(s, ret_error);
+  return err < 0 ? err
+                 : minio_env_auto_encryption(s->encryption.key_count > 0,
+                                             "needs a key in MINIO_KMS_SECRET_KEY",
+                                             &s->encryption.automatic, ret_error);
 }

@@ -24,5 +24,9 @@ void minio_env_spend_directories(const struct config *s);
 /* Adds root's key pair and the encryption key, which a file could not give in these forms. */
 _must_check_ int minio_env_add_keys(struct config *s, struct start_notes *notes,
                                     struct config_error *ret_error);
+/* Reads whether MinIO's variables ask to encrypt all objects; *ret_on is untouched if none is set.
+ * If they do and the host has no key, it refuses with the words `lack`. */
+_must_check_ int minio_env_auto_encryption(bool has_key, const char *lack, bool *ret_on,
+                                           struct config_error *e);
 
 #endif
