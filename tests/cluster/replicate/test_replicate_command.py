@@ -238,7 +238,7 @@ def test_status_waits_for_slow_drives(remotes, work):
 
         def scan_waits():
             fibers = first.admin_json("/admin/v1/support")["fibers"]
-            return re.search(r"replicate watch: in feed_read for \d{3,} ms", fibers)
+            return re.search(r"replicate watch: in watch_read_backlog for \d{3,} ms", fibers)
 
         clock.run_for(6)  # After 10 s of silence a host is offline, and no longer slow.
         # A scan that began earlier would wait anyway. So the drive is needed only after it counts as slow.
