@@ -179,6 +179,7 @@ int bench_load_run(const struct bench_load *load, struct bench_load_result *ret_
   _cleanup_free_ uint8_t *pattern = malloc(PATTERN_BYTES);
   _cleanup_free_ uint32_t *latency_us =
       calloc(MIN(load->objects * load->passes, LATENCIES_MAX), sizeof *latency_us);
+  /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): the analyzer does not know _cleanup_. */
   if (!threads || !pattern || !latency_us) return -ENOMEM;
   bench_fill(pattern, PATTERN_BYTES);
   struct load_shared s = {load, pattern, .latency_us = latency_us};

@@ -341,6 +341,7 @@ _waits_ int await_users_external(struct users *u, const struct users_external *w
 
 static void wait_answer(struct users *u, struct users_wait *w, int err,
                         struct s3_identity *identity) {
+  /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): success comes with an identity. */
   if (err == 0 && identity->expires_ms && env_wall_ms(u->o->env) >= identity->expires_ms)
     err = ERR_NOT_FOUND;
   w->found(w, err, err == 0 ? s3_identity_ref(identity) : nullptr);

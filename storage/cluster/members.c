@@ -182,7 +182,7 @@ int members_settle(struct cluster *c) {
   if (err == 0 && strcmp(map->name, c->file->name) != 0) err = ERR_NOT_FOUND;
   if (err == 0) err = cluster_map_parse(f->canonical, &first);
   if (err == 0) err = map_keep(c, first, 0);
-  if (err < 0) return err;
+  if (err != 0) return err;
   settle(c, first, map, f->layout);
   if (c->config->file)
     say_file_difference(c);
@@ -312,6 +312,7 @@ int members_open(struct cluster *c) {
   }
   int err = members_settle(c);
   if (err == ERR_NOT_FOUND)
+    /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): the analyzer does not know _cleanup_. */
     err = settle_first(c, c->layouts.newest ? c->layouts.newest->canonical : canonical);
   if (err == ERR_NOT_FOUND && c->file->host_count > 1 && !c->dry_run) {
     bootstrap_ask(c); /* The file may have been applied while this host was away. */

@@ -183,6 +183,7 @@ bool facts_add_tags(struct byte_writer *facts, struct slice query) {
                                       slice_of(plain + at, (size_t)value_len)};
     used = at + (size_t)value_len;
   }
+  /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): the analyzer does not know _cleanup_. */
   return facts_add_tag_set(facts, tags, count);
 }
 

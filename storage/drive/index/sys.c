@@ -98,7 +98,7 @@ int sys_read_identity(struct store *store, struct drive_identity *ret_identity) 
   struct slice value;
   int err = store_begin(store, false, &txn);
   if (err == 0) err = store_get(txn, STORE_SYS, slice_str(SYS_IDENTITY), &value);
-  return err < 0 ? err : identity_decode(value, ret_identity);
+  return err != 0 ? err : identity_decode(value, ret_identity);
 }
 
 /* Copies a sys record and appends a NUL. */

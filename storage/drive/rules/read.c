@@ -159,7 +159,7 @@ static int rows_of_version(struct rows_run *run, const struct index_key *prefix)
 static int rows_in_the_way(struct rows_run *run, const struct index_key *prefix) {
   const struct peer_request *req = run->req;
   _cleanup_(named_rows_close) struct named_rows it;
-  struct key_row at;
+  struct key_row at = {0};
   struct row_peek peek;
   bool withdrawn;
   int err = named_rows_open(run->txn, prefix, req->read.op_id, &it); /* Zero is ALIAS_NULL. */
