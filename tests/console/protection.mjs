@@ -82,13 +82,14 @@ async function readOnlyUser(person, page) {
   const key = await create('keys', { user: 'viewer', policy: JSON.stringify({ Statement }) });
   await person.press('Sign out');
   await person.signIn(key.access_key, key.secret_key);
-  const pages = { 'settings?': 'Versioning', 'object?key=b&': 'Metadata', 'objects?': 'Show versions' };
+  const pages = { 'settings?': 'Versioning', 'object?key=b&': 'Metadata', 'objects?': 'Download this folder' };
   for (const [place, text] of Object.entries(pages)) {
     await page.goto(`${host.console}/#${place}bucket=b-docs`);
     await person.sees(text);
     await person.settled();
     assert.equal(await page.getByRole('alert').or(person.role('button', /Upload|Save|New folder/)).count(), 0, place);
   }
+  await person.field('Show versions').waitFor({ state: 'hidden' });
   await person.drop(file('unwanted', 'x'));
   await person.sees('You do not have permission');
   await askAdmin(`keys?access_key=${key.access_key}`, 'DELETE');
