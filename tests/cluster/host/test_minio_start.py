@@ -335,7 +335,7 @@ def test_drives_of_an_earlier_start_stay_as_they_are(work):
         with Container(work, BINARY, "server", work / "d", key=first.key, **env, **state).running() as later:
             assert later.buckets() == []
     assert "first started without them: MINIO_ROOT_" in later.log_text()
-    encrypting = later.env | {"MINIO_KMS_SECRET_KEY": f"key:{'A' * 43}=", "MINIO_KMS_AUTO_ENCRYPTION": "on"}
+    encrypting = first.env | {"MINIO_KMS_SECRET_KEY": f"key:{'A' * 43}=", "MINIO_KMS_AUTO_ENCRYPTION": "on"}
     assert "nothing would be encrypted" in kofn(*later.command[1:], env=encrypting, ends=2, timeout=60)
     (work / "d").rename(work / "away")
     (work / "d").mkdir()
