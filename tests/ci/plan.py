@@ -17,7 +17,7 @@ from typing import NamedTuple
 
 # The last commit of main that has passed `.ci/run`. A clone without commits of its own checks all changes since then,
 # so an old value only costs time.
-LANDED = "0560877d"
+LANDED = "c8c72742"
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
 SHARED = ("tests/cluster/bed", "tests/proof", "tests/manual", "tests/bench")  # Other folders import their modules.
